@@ -2,7 +2,9 @@ using Kcore.Contracts;
 
 namespace Kcore.Transfers;
 
-/// <summary>Receives what a job says besides its result. A job calls it from one thread, and calls it regularly for as long as it makes progress.</summary>
+/// <summary>
+/// Receives what a job says besides its result. A job makes one call at a time, and calls it regularly for as long as it makes progress.
+/// </summary>
 public interface IReport
 {
     /// <summary>Reports the state of a transfer. The next call replaces it.</summary>
@@ -19,6 +21,20 @@ public interface IReport
 
     /// <summary>Reports a problem that does not end the job.</summary>
     void Warn(string text);
+}
+
+/// <summary>The report of one of several jobs that run at once.</summary>
+internal sealed class TurnReport(IReport shared, OutputTurn turn) : IReport
+{
+    public void Progress(TransferProgress progress) => turn.Show(() => shared.Progress(progress));
+
+    public void Activity(string text) => turn.Show(() => shared.Activity(text));
+
+    public void Waiting(string text) => turn.Show(() => shared.Waiting(text));
+
+    public void Note(string text) => turn.Write(() => shared.Note(text));
+
+    public void Warn(string text) => turn.Write(() => shared.Warn(text));
 }
 
 public static class Reports

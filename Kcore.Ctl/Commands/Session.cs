@@ -8,6 +8,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Typos;
 using Kcore.Ctl.Output;
+using Kcore.Transfers;
 using Kcore.Transfers.Formats;
 
 namespace Kcore.Ctl.Commands;
@@ -21,6 +22,12 @@ internal sealed record Session(Surroundings Surroundings, OutputFormat Format, K
     public bool IsWide => Format == OutputFormat.Wide;
 
     public bool IsText => Format is OutputFormat.Table or OutputFormat.Wide;
+
+    /// <summary>Returns the session for work that runs beside other work.</summary>
+    public Session In(OutputTurn turn) => this with
+    {
+        Surroundings = Surroundings with { Out = new TurnWriter(Out, turn), Error = new TurnWriter(Surroundings.Error, turn) },
+    };
 
     public TimeText Times => new(Surroundings.Time.GetUtcNow(), IsWide);
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.ExceptionServices;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Transfers.Shares;
@@ -10,6 +11,9 @@ namespace Kcore.Transfers.Backups;
 /// <param name="Vms">Null means all VMs of the cluster.</param>
 public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
 {
+    /// <summary>Each node sends one VM at a time. With a <see cref="Limit"/>, only one node sends.</summary>
+    private const int NodesAtOnce = 4;
+
     /// <summary>Allows a directory that is on the system disk and has no backups yet.</summary>
     public bool IsNew { get; init; }
 
@@ -32,24 +36,44 @@ public sealed record BackupJob(string Directory, ImmutableArray<string>? Vms)
     public BackupOutcome Run(TransferContext context)
     {
         ImmutableArray<string> wanted = Vms ?? [.. BackupDescription.ClusterVms(context.Client).Select(vm => vm.Name)];
+        ImmutableArray<VmSummary> listed = wanted.Length > 1 ? context.Client.Vms() : [];
+        ILookup<string, string> nodes = listed.ToLookup(vm => vm.Name, vm => vm.Node, StringComparer.Ordinal);
         string? cluster = context.Client.GetStatus().Value.ClusterId;
         string directory = BackupDirectory.Open(ShareMount.PathOf(context, Directory), IsNew, context.Report.Warn);
         NfsLockProbe.Check(context, directory);
         List<MadeBackup> made = [];
         List<VmFailure> failed = [];
-        foreach (string vm in wanted)
+        ExceptionDispatchInfo? end = null;
+        var backups = new OrderedWork<string, MadeBackup>(wanted, BackUp)
+        {
+            AtOnce = Limit is null ? NodesAtOnce : 1,
+            Excludes = (earlier, vm) => nodes[earlier].FirstOrDefault() == nodes[vm].FirstOrDefault(),
+            EndsAll = failure => !ConcernsOneVm(failure),
+        };
+        foreach ((string vm, Func<MadeBackup> result) in backups.Run())
         {
             try
             {
-                made.Add(new VmBackup(context, this, vm, directory, cluster).Run());
+                made.Add(result());
             }
-            catch (ProblemException failure) when (wanted.Length > 1 && failure.Kind == FailureKind.Request)
+            catch (ProblemException failure) when (ConcernsOneVm(failure))
             {
                 failed.Add(new VmFailure(vm, failure.Problem));
             }
+            catch (Exception failure)
+            {
+                // The other backups must remove what they have not finished.
+                end ??= ExceptionDispatchInfo.Capture(failure);
+            }
         }
 
+        end?.Throw();
         return new BackupOutcome([.. made], [.. failed]);
+
+        MadeBackup BackUp(string vm, OutputTurn turn) =>
+            new VmBackup(context with { Report = new TurnReport(context.Report, turn) }, this, vm, directory, cluster).Run();
+
+        bool ConcernsOneVm(Exception failure) => wanted.Length > 1 && failure is ProblemException { Kind: FailureKind.Request };
     }
 }
 

@@ -42,16 +42,18 @@ public sealed class RestoreVmTests
         string file = Path.GetTempFileName();
         File.WriteAllText(
             file, "- {kind: VM, metadata: {name: app}, spec: {targetNode: node-c}}\n- {kind: VM, metadata: {name: web-01}, spec: {targetNode: node-a}}");
-        int posts = 0;
-        using var daemon = new FakeDaemon(request => request.StartsWith("GET", StringComparison.Ordinal)
+        FakeDaemon? serving = null;
+        using FakeDaemon daemon = serving = new FakeDaemon(request => request.StartsWith("GET", StringComparison.Ordinal)
             ? Reply("""[{"id":"3","name":"node-c","address":"192.0.2.3","status":"dead","role":"voter","vxlanDisabled":false,"networks":0,"version":"1"}]""")
-            : posts++ == 0 ? Reply(Samples.Problem("Unavailable"), 503) : Reply(Samples.VmCreated));
+            : serving!.LastBody.Contains("node-c", StringComparison.Ordinal) ? Reply(Samples.Problem("Unavailable"), 503)
+            : Reply(Samples.VmCreated));
         using var kctl = new Kctl();
 
         ExitCode code = kctl.Invoke(daemon.Path, "apply", "-f", file);
 
         File.Delete(file);
-        Assert.Equal((ExitCode.Partial, 2), (code, posts));
+        Assert.Equal(ExitCode.Partial, code);
+        Assert.Single(daemon.Requests, "POST /v1/vms?update=true");
         Assert.Contains("created VM 'web-01'", kctl.Out, StringComparison.Ordinal);
         Assert.Contains("VM 'app' on node node-c", kctl.Error, StringComparison.Ordinal);
     }

@@ -45,12 +45,34 @@ public sealed class SeveralVmsTests
     public void After_a_lost_connection_the_sent_requests_get_their_receipts_and_no_other_is_sent()
     {
         string[] names = [.. Enumerable.Range(1, 40).Select(number => $"v{number}")];
-        using FakeDaemon daemon = DaemonOf((vm, _) => vm == "v1" ? [] : Receipt(vm));
+        using FakeDaemon daemon = DaemonOf((_, _) => []);
+        byte[] refusal = Reply(Samples.Problem("NotFound"), 404);
+        using FakeDaemon flaky = DaemonOf((vm, _) => vm switch { "v1" => [], "v2" => refusal, _ => Receipt(vm) });
 
-        (ExitCode code, string output, _) = Kctl.Run(daemon.Path, ["delete", "vm", .. names, "-o", "name"]);
+        Assert.Equal(ExitCode.NotReachable, Kctl.Run(daemon.Path, ["delete", "vm", .. names]).Code);
+        (ExitCode code, string output, string error) = Kctl.Run(flaky.Path, "delete", "vm", "v1", "v2", "v3", "-o", "name");
 
-        Assert.Equal((ExitCode.NotReachable, 32), (code, daemon.Requests.Count));
-        Assert.Equal(string.Join('\n', names[1..32]) + "\n", output);
+        Assert.Equal(32, daemon.Requests.Count);
+        Assert.Equal((ExitCode.NotReachable, "v3\n"), (code, output));
+        Assert.Contains("VM 'v2': it is so", error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_hung_guest_does_not_delay_the_requests_behind_it()
+    {
+        string[] names = [.. Enumerable.Range(1, 100).Select(number => $"v{number}")];
+        using var others = new CountdownEvent(names.Length - 1);
+        using FakeDaemon daemon = DaemonOf((vm, _) =>
+        {
+            if (vm != "v1")
+            {
+                others.Signal();
+            }
+
+            return vm != "v1" || others.Wait(Limit) ? Receipt(vm) : [];
+        });
+
+        Assert.Equal(ExitCode.Done, Kctl.Run(daemon.Path, ["stop", "vm", .. names]).Code);
     }
 
     [Fact]

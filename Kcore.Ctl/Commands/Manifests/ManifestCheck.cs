@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Arguments;
+using Kcore.Transfers;
 using Kcore.Transfers.Clones;
 using Kcore.Transfers.Manifests;
 
@@ -20,11 +21,17 @@ internal sealed class ManifestCheck(Session session, bool updates)
         byte[][] planned = networks.IsEmpty ? [] : Plan(networks);
         HashSet<string> missing = [.. planned.Select(p => Replies.Read(p, Replies.Json.ChangeReceipt)).Where(r => r.Verb == "would create").Select(r => r.Name)];
         CheckDistinct(manifests.OfType<Manifest.Vm>());
+        var vms = new OrderedWork<Manifest.Vm, byte[]>(
+            [.. manifests.OfType<Manifest.Vm>()], (vm, turn) => Check(session.In(turn), vm, missing))
+        {
+            AtOnce = ManifestRun.VmsAtOnce,
+            EndsAll = _ => true,
+        };
         return
         [
             .. planned,
             .. manifests.OfType<Manifest.Group>().Select(g => Check(g, () => session.Client.CreateGroup(g.Request, updates, dryRun: true))),
-            .. manifests.OfType<Manifest.Vm>().Select(vm => Check(vm, missing)),
+            .. vms.Run().Select(check => check.Result()),
             .. manifests.OfType<Manifest.Backup>().Select(b => Check(b, () => session.Client.CreateSchedule(b.Request, updates, dryRun: true))),
         ];
     }
@@ -84,7 +91,7 @@ internal sealed class ManifestCheck(Session session, bool updates)
     }
 
     /// <param name="missing">The networks that would be created before the VM.</param>
-    private byte[] Check(Manifest.Vm vm, HashSet<string> missing)
+    private byte[] Check(Session own, Manifest.Vm vm, HashSet<string> missing)
     {
         ImmutableArray<string> planned = [.. (vm.Request.Nics ?? []).Select(n => n.Network).OfType<string>().Where(missing.Contains)];
         var dryRun = new DryRun { Update = updates, PlannedDisk = vm.From is not null, PlannedNetworks = planned };
@@ -93,7 +100,7 @@ internal sealed class ManifestCheck(Session session, bool updates)
         {
             CreateVmRequest request = vm.From is null ? given : CloneJob.RequestFor(session.Client, vm.From, given);
             return LongRequest.Run(
-                session, $"VM '{vm.Name}'", ("nothing was changed", Remedy.ListVms),
+                own, $"VM '{vm.Name}'", ("nothing was changed", Remedy.ListVms),
                 show => session.Client.CreateVm(request, dryRun, show)).Json;
         }
         catch (ProblemException failure)

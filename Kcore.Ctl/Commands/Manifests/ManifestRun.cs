@@ -6,16 +6,20 @@ using Kcore.Contracts;
 using Kcore.Ctl.Commands.Arguments;
 using Kcore.Ctl.Commands.Vms;
 using Kcore.Ctl.Output;
+using Kcore.Transfers;
 using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands.Manifests;
 
 /// <summary>
-/// Creates or deletes the objects of several manifests one after another. The first error ends the command. The user can safely repeat the command, because
-/// existing objects are reported as <c>unchanged</c>.
+/// Creates or deletes the objects of several manifests in order. Independent VMs are changed at the same time. No change begins after an
+/// error. The user can safely repeat the command, because existing objects are reported as <c>unchanged</c>.
 /// </summary>
 internal sealed class ManifestRun(Session session)
 {
+    /// <summary>More creations would only compete for the drives.</summary>
+    public const int VmsAtOnce = 4;
+
     /// <summary>The names of the VMs that are being created.</summary>
     private ImmutableArray<string> _vms = [];
 
@@ -43,10 +47,13 @@ internal sealed class ManifestRun(Session session)
             return InTurn(ordered, Create);
         }
 
-        Queue<byte[]> planned;
+        Dictionary<Manifest, byte[]> planned = new(ReferenceEqualityComparer.Instance);
         try
         {
-            planned = new Queue<byte[]>(new ManifestCheck(session, Updates).Run(ordered));
+            foreach ((Manifest manifest, byte[] plan) in ordered.Zip(new ManifestCheck(session, Updates).Run(ordered)))
+            {
+                planned[manifest] = plan;
+            }
         }
         catch (ProblemException failure) when (failure.ExitCode == ExitCode.Unavailable)
         {
@@ -54,24 +61,24 @@ internal sealed class ManifestRun(Session session)
             throw;
         }
 
-        return InTurn(ordered, IsDry ? manifest => Changed(manifest, planned.Dequeue()) : Create);
+        return InTurn(ordered, IsDry ? (manifest, own) => Changed(own, manifest, planned[manifest]) : Create);
     }
 
-    public void Delete(ImmutableArray<Manifest> manifests, bool force) => InTurn(InOrder(manifests).Reverse(), manifest =>
+    public void Delete(ImmutableArray<Manifest> manifests, bool force) => InTurn(InOrder(manifests).Reverse(), (manifest, own) =>
     {
         try
         {
-            return manifest switch
+            return Changed(own, manifest, manifest switch
             {
-                Manifest.Network { Request: var network } => Changed(manifest, session.Client.DeleteNetwork(network.Name, network.TargetNode).Json),
-                Manifest.Backup => Changed(manifest, session.Client.DeleteSchedule(manifest.Name).Json),
-                Manifest.Group => Changed(manifest, session.Client.DeleteGroup(manifest.Name).Json),
-                _ => Changed(manifest, session.Client.DeleteVm(manifest.Name, force).Json),
-            };
+                Manifest.Network { Request: var network } => own.Client.DeleteNetwork(network.Name, network.TargetNode).Json,
+                Manifest.Backup => own.Client.DeleteSchedule(manifest.Name).Json,
+                Manifest.Group => own.Client.DeleteGroup(manifest.Name).Json,
+                _ => own.Client.DeleteVm(manifest.Name, force).Json,
+            });
         }
         catch (ProblemException failure) when (failure.Problem.Code == ErrorCode.NotFound)
         {
-            session.Surroundings.Error.WriteLine(Printable.Of($"{manifest.Kind} '{manifest.Name}' is not there"));
+            own.Surroundings.Error.WriteLine(Printable.Of($"{manifest.Kind} '{manifest.Name}' is not there"));
             return null;
         }
     });
@@ -124,38 +131,38 @@ internal sealed class ManifestRun(Session session)
 
     private static VmReceipt ReceiptOf(byte[] json) => VmReceipts.Read(Reply.Of(json, Replies.Json.VmReceipt));
 
-    private Outcome Create(Manifest manifest)
+    private Outcome Create(Manifest manifest, Session own)
     {
         if (manifest is Manifest.Vm { RenamedFrom: { } former })
         {
-            VmReceipts.Warn(session, VmReceipts.Read(RenameVm.Send(session, former, manifest.Name)));
+            VmReceipts.Warn(own, VmReceipts.Read(RenameVm.Send(own, former, manifest.Name)));
         }
 
-        return Changed(manifest, manifest switch
+        return Changed(own, manifest, manifest switch
         {
-            Manifest.Network { Request: var network } => session.Client.CreateNetwork(network, Updates).Json,
-            Manifest.Vm { From: { } source, Request: var copy } => CloneVm.Send(session, source, copy, allowSpoofing: null).Json,
-            Manifest.Vm { Request: var vm } => CreateVm.Send(session, vm, Updates).Json,
-            Manifest.Backup { Request: var backup } => session.Client.CreateSchedule(backup, Updates).Json,
-            Manifest.Group { Request: var group } => session.Client.CreateGroup(group, Updates).Json,
+            Manifest.Network { Request: var network } => own.Client.CreateNetwork(network, Updates).Json,
+            Manifest.Vm { From: { } source, Request: var copy } => CloneVm.Send(own, source, copy, allowSpoofing: null).Json,
+            Manifest.Vm { Request: var vm } => CreateVm.Send(own, vm, Updates).Json,
+            Manifest.Backup { Request: var backup } => own.Client.CreateSchedule(backup, Updates).Json,
+            Manifest.Group { Request: var group } => own.Client.CreateGroup(group, Updates).Json,
             _ => throw new InvalidOperationException($"{manifest.GetType().Name} is not handled"),
         });
     }
 
     /// <param name="body">The receipt in the JSON of the daemon.</param>
-    private Outcome Changed(Manifest manifest, byte[] body)
+    private Outcome Changed(Session own, Manifest manifest, byte[] body)
     {
         if (manifest is not Manifest.Vm)
         {
             ChangeReceipt change = Replies.Read(body, Replies.Json.ChangeReceipt);
-            foreach (string warning in session.IsText ? change.Warnings ?? [] : [])
+            foreach (string warning in own.IsText ? change.Warnings ?? [] : [])
             {
-                session.Surroundings.Error.WriteLine(Printable.Of($"Warning: {manifest.Kind} '{manifest.Name}': {warning}"));
+                own.Surroundings.Error.WriteLine(Printable.Of($"Warning: {manifest.Kind} '{manifest.Name}': {warning}"));
             }
 
-            if (session.IsText)
+            if (own.IsText)
             {
-                Receipts.WarnUnmatched(session, change, _vms);
+                Receipts.WarnUnmatched(own, change, _vms);
             }
 
             return new Outcome(manifest, Receipts.TextOf(change), body);
@@ -168,7 +175,7 @@ internal sealed class ManifestRun(Session session)
             body = JsonSerializer.SerializeToUtf8Bytes(receipt, Replies.Json.VmReceipt);
         }
 
-        VmReceipts.Warn(session, receipt);
+        VmReceipts.Warn(own, receipt);
         string verb = (IsDry, receipt.Verb) switch
         {
             (true, "created") => "would create",
@@ -178,20 +185,32 @@ internal sealed class ManifestRun(Session session)
         return new Outcome(manifest, VmText.TextOf(receipt with { Verb = verb }), body, IsDry || verb == "deleted" ? null : VmReceipts.FailureOf(receipt));
     }
 
-    /// <param name="change">Returns null if there was nothing to do.</param>
-    private ImmutableArray<Outcome> InTurn(IEnumerable<Manifest> manifests, Func<Manifest, Outcome?> change)
+    /// <summary>Whether a VM needs no other VM of the file, and takes no address that one of them could get first.</summary>
+    private static bool IsIndependent(Manifest manifest) =>
+        manifest is Manifest.Vm { From: null, RenamedFrom: null, Request: { After: null, Apart: null } request }
+        && (request.Nics ?? []).All(nic => string.IsNullOrWhiteSpace(nic.Ip));
+
+    /// <param name="change">Gets the session for its output. Returns null if there was nothing to do.</param>
+    private ImmutableArray<Outcome> InTurn(IEnumerable<Manifest> manifests, Func<Manifest, Session, Outcome?> change)
     {
-        ImmutableArray<Outcome>.Builder done = ImmutableArray.CreateBuilder<Outcome>();
-        foreach (Manifest manifest in manifests)
+        var changes = new OrderedWork<Manifest, Outcome?>([.. manifests], (manifest, turn) => change(manifest, session.In(turn)))
         {
-            Outcome? outcome;
+            AtOnce = VmsAtOnce,
+            Excludes = (earlier, later) => !IsIndependent(earlier) || !IsIndependent(later) || earlier.Name == later.Name,
+            EndsAll = _ => true,
+        };
+        ImmutableArray<Outcome>.Builder done = ImmutableArray.CreateBuilder<Outcome>();
+        List<ProblemException> failures = [];
+        foreach ((Manifest manifest, Func<Outcome?> result) in changes.Run())
+        {
+            Outcome? outcome = null;
             try
             {
-                outcome = change(manifest);
+                outcome = result();
             }
             catch (ProblemException failure)
             {
-                throw done.Count > 0 && !session.IsText ? With(manifest.Locate(failure), done) : manifest.Locate(failure);
+                failures.Add(manifest.Locate(failure));
             }
 
             if (outcome is null)
@@ -206,10 +225,16 @@ internal sealed class ManifestRun(Session session)
                 session.Out.Flush();
             }
 
-            if (outcome.Failure is { } late)
+            if (outcome.Failure is not null)
             {
-                throw session.IsText ? late : With(late, done);
+                failures.Add(outcome.Failure);
+                changes.End();
             }
+        }
+
+        if (failures.Count > 0)
+        {
+            throw Combined(failures, session.IsText ? [] : done);
         }
 
         if (session.Format == OutputFormat.Name)
@@ -227,7 +252,12 @@ internal sealed class ManifestRun(Session session)
         return done.ToImmutable();
     }
 
-    /// <summary>Adds the completed changes to an error. The command prints its JSON or YAML only if all changes succeed, so the error must list them.</summary>
-    private static ProblemException With(ProblemException failure, IEnumerable<Outcome> done) => failure.With(
-        failure.Problem with { Details = [.. failure.Problem.Details.OrEmpty(), .. done.Select(o => $"done before: {o.Text}")] });
+    /// <summary>The command prints its JSON or YAML only if all changes succeed, so the first error lists those that are done.</summary>
+    private static ProblemException Combined(List<ProblemException> failures, IEnumerable<Outcome> done)
+    {
+        Problem first = failures[0].Problem;
+        IEnumerable<string> others = failures.Skip(1).Select(failure => $"also failed: {failure.Problem.Message}");
+        IEnumerable<string> changes = done.Select(outcome => $"done before: {outcome.Text}");
+        return failures[0].With(first with { Details = [.. first.Details.OrEmpty(), .. others, .. changes] });
+    }
 }

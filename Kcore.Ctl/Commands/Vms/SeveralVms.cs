@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Output;
+using Kcore.Transfers;
 
 namespace Kcore.Ctl.Commands.Vms;
 
@@ -51,6 +52,11 @@ internal sealed class SeveralVms(Session session, Func<string, Reply<VmReceipt>>
             session.PrintDocument(_documents);
         }
 
+        if (end?.SourceException is ProblemException lost && _failures.Count > 0)
+        {
+            throw lost.With(lost.Problem with { Details = [.. lost.Problem.Details.OrEmpty(), .. FailureOf(names).Problem.Details] });
+        }
+
         end?.Throw();
         WaitForAll(names);
         return _failures.Count == 0 ? ExitCode.Done : throw FailureOf(names);
@@ -64,21 +70,17 @@ internal sealed class SeveralVms(Session session, Func<string, Reply<VmReceipt>>
     /// </summary>
     private ExceptionDispatchInfo? ChangeAll(string[] names)
     {
-        Queue<string> unsent = new(names);
-        Queue<(string Name, Task<Reply<VmReceipt>> Answer)> sent = [];
-        ExceptionDispatchInfo? end = null;
-        while (unsent.Count + sent.Count > 0)
+        var requests = new OrderedWork<string, Reply<VmReceipt>>(names, (name, _) => change(name))
         {
-            while (unsent.Count > 0 && sent.Count < (IsOneAtATime ? 1 : RequestsMax))
-            {
-                string next = unsent.Dequeue();
-                sent.Enqueue((next, Send(next)));
-            }
-
-            (string name, Task<Reply<VmReceipt>> answer) = sent.Dequeue();
+            AtOnce = IsOneAtATime ? 1 : RequestsMax,
+            EndsAll = failure => failure is not ProblemException problem || !ConcernsOneVm(problem),
+        };
+        ExceptionDispatchInfo? end = null;
+        foreach ((string name, Func<Reply<VmReceipt>> answer) in requests.Run())
+        {
             try
             {
-                Print(Receive(name, answer.GetAwaiter().GetResult));
+                Print(Receive(name, answer));
             }
             catch (ProblemException failure) when (ConcernsOneVm(failure))
             {
@@ -87,15 +89,11 @@ internal sealed class SeveralVms(Session session, Func<string, Reply<VmReceipt>>
             catch (Exception failure) when (failure is ProblemException or OperationCanceledException)
             {
                 end ??= ExceptionDispatchInfo.Capture(failure);
-                unsent.Clear();
             }
         }
 
         return end;
     }
-
-    private Task<Reply<VmReceipt>> Send(string name) =>
-        Task.Factory.StartNew(() => change(name), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     private Reply<VmReceipt> Receive(string name, Func<Reply<VmReceipt>> answer)
     {

@@ -49,19 +49,39 @@ public sealed class DrainMovesTests : IVmMover
     }
 
     [Fact]
-    public async Task Cancelling_undoes_the_present_move_and_begins_no_other()
+    public async Task Two_VMs_move_at_once_and_cancelling_undoes_both()
+    {
+        TaskCompletionSource begun = new(), moving = new();
+        _move = _ => _moves.Count switch
+        {
+            1 => moving.Task,
+            2 => Task.WhenAll(Task.FromResult(begun.TrySetResult()), moving.Task),
+            3 => Task.CompletedTask,
+            _ => Task.FromResult(moving.TrySetException(new RefusedException(ErrorCode.FailedPrecondition, "undone"))),
+        };
+        DaemonTask task = Start(new DrainRequest());
+        await begun.Task;
+
+        await task.CancelAsync(default);
+
+        Assert.Equal(["db@node-a to node-a", "web@node-a to node-a"], _moves[2..].Order(StringComparer.Ordinal));
+        Assert.Equal(("cancelled", "node node-a still has 2 of 2 VMs"), (task.Info.State, task.Info.Problem?.Message));
+    }
+
+    [Fact]
+    public async Task With_a_limit_one_VM_moves_at_a_time_and_cancelling_begins_no_other()
     {
         TaskCompletionSource begun = new(), moving = new();
         _move = vm => vm == "db"
             ? Task.WhenAll(Task.FromResult(begun.TrySetResult()), moving.Task)
             : Task.FromResult(moving.TrySetException(new RefusedException(ErrorCode.FailedPrecondition, "undone")));
-        DaemonTask task = Start(new DrainRequest());
+        DaemonTask task = Start(new DrainRequest { BytesPerSecond = 5 });
         await begun.Task;
         Assert.Equal("moving VM 'db' (1 of 2)", task.Info.Step);
 
         await task.CancelAsync(default);
 
-        Assert.Equal(["db to any, draining", "db@node-a to node-a"], _moves);
+        Assert.Equal(["db to any, draining, 5", "db@node-a to node-a"], _moves);
         Assert.Equal(("cancelled", "node node-a still has 2 of 2 VMs"), (task.Info.State, task.Info.Problem?.Message));
     }
 
