@@ -15,6 +15,8 @@ public sealed partial class KcoreClient
     public Reply<VmReceipt> CreateVm(CreateVmRequest request, DryRun dryRun, Action<VmProgress>? onProgress = null) =>
         FollowVm(dryRun.AddTo(Routes.Vms), Body(request, Json.CreateVmRequest), onProgress);
 
+    public Reply<VmSpecReport> ListVmSpecs() => Get(Routes.VmSpecs, Json.VmSpecReport);
+
     public Reply<VmDetail> GetVm(string vm) => Get(Paths.Vm(vm), Json.VmDetail);
 
     public Reply<VmReceipt> SetVm(string vm, SetVmRequest request) => Patch(Paths.Vm(vm), Body(request, Json.SetVmRequest), Json.VmReceipt);

@@ -71,6 +71,7 @@ namespace Kcore.Contracts;
 [JsonSerializable(typeof(MoveVmRequest))]
 [JsonSerializable(typeof(ImmutableArray<VmSummary>))]
 [JsonSerializable(typeof(VmDetail))]
+[JsonSerializable(typeof(VmSpecReport))]
 [JsonSerializable(typeof(VmReceipt))]
 [JsonSerializable(typeof(VmPing))]
 [JsonSerializable(typeof(VmDiagnosis))]

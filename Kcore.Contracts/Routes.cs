@@ -37,6 +37,8 @@ public static class Routes
 
     public const string Vms = "/v1/vms";
 
+    public const string VmSpecs = "/v1/vm-specs";
+
     /// <summary>Suffix of a VM's path.</summary>
     public const string Start = "/start";
 

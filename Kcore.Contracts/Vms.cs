@@ -247,6 +247,13 @@ public sealed record VmDiskInfo(string Path, long SizeBytes, long UsedBytes, str
     public string? Reason { get; init; }
 }
 
+/// <param name="Spec">As <see cref="VmDetail.Spec"/>.</param>
+public sealed record VmSpecInfo(string Name, string Node, CreateVmRequest? Spec);
+
+/// <param name="Vms">Sorted by name.</param>
+/// <param name="Missing">The nodes that did not answer, each with the reason.</param>
+public sealed record VmSpecReport(ImmutableArray<VmSpecInfo> Vms, ImmutableArray<string> Missing);
+
 /// <summary>Whether the guest answers a ping, or ARP for a learnt address. <c>kctl --wait</c> asks until it does.</summary>
 /// <param name="Address">The address that was asked, which is that of the first NIC. Null while it is not known.</param>
 /// <param name="State">Same values as in <see cref="VmSummary"/>. A VM that does not run cannot answer.</param>

@@ -51,7 +51,8 @@ internal static class ApiServices
     public static IServiceCollection AddApi(this IServiceCollection services, DaemonOptions options)
     {
         services
-            .AddSingleton(p => new ForwardedRequests(node => p.GetRequiredService<CatalogHub>().Current.Current.NameOf(node)))
+            .AddSingleton(p => new ForwardedRequests(
+                node => p.GetRequiredService<CatalogHub>().Current.Current.NameOf(node), p.GetRequiredService<TimeProvider>()))
             .AddSingleton<IConnectionListenerFactory>(p => p.GetRequiredService<ForwardedRequests>())
             .AddSingleton<ReplicaStreams>()
             .AddSingleton<WebRequests>()
@@ -110,6 +111,7 @@ internal static class ApiServices
             .AddSingleton<IVmMover>(p => p.GetRequiredService<MoveTasks>())
             .AddSingleton<VmCreation>()
             .AddSingleton<DiskLists>()
+            .AddSingleton<SpecLists>()
             .AddSingleton<StorageLists>()
             .AddSingleton<SnapshotPlaces>()
             .AddSingleton<NetworkChanges>()

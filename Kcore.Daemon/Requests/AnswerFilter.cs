@@ -20,6 +20,16 @@ internal static class Shown
     public static AnswerFilter Vm => (sight, vm) =>
         Edit(GroupFilter.EditVm)(sight, sight.Account.Role == Role.Viewer ? WithoutSecrets(vm) : vm);
 
+    public static AnswerFilter Specs => (sight, report) =>
+    {
+        if (sight.Account.Role == Role.Viewer)
+        {
+            Items(report["vms"]).ForEach(vm => WithoutSecrets(vm));
+        }
+
+        return Edit((_, _) => Keep(sight, report["vms"], "name"))(sight, report);
+    };
+
     public static AnswerFilter Images => (_, all) => WithShownUrls(all);
 
     public static AnswerFilter Disks => Edit((sight, report) => Keep(sight, report["disks"], disk => (string?)(disk["vm"] ?? disk["formerVm"])));

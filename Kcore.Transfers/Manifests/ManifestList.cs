@@ -41,12 +41,13 @@ public static class ManifestList
         }
     }
 
-    /// <summary>Adds VMs to a list. Asks for each VM separately, because only its own node knows the request that created it.</summary>
+    /// <summary>Adds VMs to a list.</summary>
     /// <param name="reply">The reply with all VMs, or with some of them.</param>
     /// <param name="warn">Receives a message for each VM whose node does not answer. Its element has no <c>spec</c>.</param>
     public static void AddVms(KcoreClient client, Reply<ImmutableArray<VmSummary>> reply, JsonArray list, Action<string> warn)
     {
         ImmutableArray<VmSummary> vms = reply.Value;
+        var specs = new VmSpecs(client);
         foreach ((JsonNode? row, VmSummary vm) in JsonNode.Parse(reply.Json)!.AsArray().Zip(vms))
         {
             list.Add((JsonNode)Manifest("VM", row!.AsObject(), SpecOf(vm)));
@@ -56,7 +57,7 @@ public static class ManifestList
         {
             try
             {
-                return Vm(client, $"{vm.Name}@{vm.Node}")["spec"];
+                return specs.Of(vm);
             }
             catch (ProblemException failure)
             {
@@ -73,7 +74,7 @@ public static class ManifestList
         return Manifest("VM", detail["summary"]!.AsObject(), detail["spec"]);
     }
 
-    private static JsonObject Vm(KcoreClient client, string name)
+    internal static JsonObject Vm(KcoreClient client, string name)
     {
         Reply<VmDetail> reply = client.GetVm(name);
         _ = reply.Value;

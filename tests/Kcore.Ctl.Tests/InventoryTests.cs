@@ -45,6 +45,8 @@ public sealed class InventoryTests
             "GET /v1/nodes" => Samples.Nodes,
             "GET /v1/networks" => Samples.Networks.Replace("vxlan", networkType, StringComparison.Ordinal),
             "GET /v1/vms" => $"[{vms}]",
+            "GET /v1/vm-specs" =>
+                """{"vms":[{"name":"web-01","node":"node-b","spec":{"name":"web-01","disks":[{"image":"debian-12"}]}}],"missing":[]}""",
             _ when line.EndsWith("/ping", StringComparison.Ordinal) => Samples.VmPing(!line.Contains("silent", StringComparison.Ordinal)),
             _ => Samples.VmDetail,
         }));

@@ -67,6 +67,18 @@ public sealed class ManifestListTests
     }
 
     [Fact]
+    public void One_request_gets_the_specs_of_all_VMs()
+    {
+        string specs = $$"""{"vms":[{"name":"web-01","node":"node-a","spec":{{Spec}}}],"missing":[]}""";
+        using var daemon = new FakeDaemon(request => request == "GET /v1/vm-specs" ? Reply(specs) : Answer(request));
+
+        string text = Kctl.Run(daemon.Path, "get", "vms", "-o", "yaml").Out;
+
+        Assert.Equal(["GET /v1/vms", "GET /v1/vm-specs"], daemon.Requests);
+        Assert.Equal(Kctl.Against(Answer, "get", "vms", "-o", "yaml").Out, text);
+    }
+
+    [Fact]
     public void JSON_stays_the_answer_of_the_daemon()
     {
         string text = Kctl.Against(request => Reply(request.Contains("specs", StringComparison.Ordinal) ? "[]" : Samples.Networks), "get", "networks", "-o", "json").Out;
@@ -78,6 +90,7 @@ public sealed class ManifestListTests
         request.Contains("/v1/networks", StringComparison.Ordinal) ? Networks
         : request.Contains("/v1/backups", StringComparison.Ordinal) ? Backups
         : request.Contains("/v1/groups", StringComparison.Ordinal) ? """[{"name":"web","nics":1,"spec":{"name":"web","members":["web-*"]}}]"""
+        : request.Contains("/v1/vm-specs", StringComparison.Ordinal) ? """{"vms":[],"missing":["node node-a: no such resource"]}"""
         : request.Contains("/v1/vms/", StringComparison.Ordinal) ? Samples.VmDetail.Replace("\"warnings\":[]", $"\"warnings\":[],\"spec\":{Spec}", StringComparison.Ordinal)
         : $"[{Samples.Vm("web-01")}]");
 }

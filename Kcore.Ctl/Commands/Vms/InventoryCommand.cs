@@ -5,6 +5,7 @@ using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Ctl.Commands.Help;
 using Kcore.Ctl.Output;
+using Kcore.Transfers.Manifests;
 
 namespace Kcore.Ctl.Commands.Vms;
 
@@ -51,7 +52,6 @@ internal static class InventoryCommand
         ImmutableArray<string> entrance = remote.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? [JumpOf(remote)] : [];
         bool reachesGuests = (remote.Length == 0 || !entrance.IsEmpty) && !nodes.Any(n => n.Name == serving && (n.Witness == true || n.VxlanDisabled));
 
-
         // Viewers and operators have no login on a host.
         bool isLimited = HttpsEndpoint.IsAddress(remote) && client.WhoAmI().Value.Role != "admin";
         ImmutableArray<string> JumpsTo(VmSummary vm) => jump is not null ? [jump]
@@ -59,7 +59,8 @@ internal static class InventoryCommand
             : reachesGuests && (vm.Node == serving || vm.Networks is not [var first, ..] || !nat.Contains(first)) ? entrance
             : [.. entrance, .. nodes.Where(n => n.Name == vm.Node).Take(1).Select(n => $"root@{n.HostAddress ?? n.Address}")];
 
-        return [.. from vm in client.Vms() where HasAddress(client, vm) select new InventoryVm(vm, UserOf(client, vm), JumpsTo(vm))];
+        var specs = new VmSpecs(client);
+        return [.. from vm in client.Vms() where HasAddress(client, vm) select new InventoryVm(vm, UserOf(specs, vm), JumpsTo(vm))];
     }
 
     /// <summary>The lease of a guest that does not answer may have gone to another computer, on which no playbook may run.</summary>
@@ -67,10 +68,10 @@ internal static class InventoryCommand
         && (vm.AddressLearnt != true
             || (AskNodeOf(vm, () => client.PingVm($"{vm.Name}@{vm.Node}").Value) is { Answers: true } ping && ping.Address == vm.Address));
 
-    private static string? UserOf(KcoreClient client, VmSummary vm) =>
-        SshCommand.UserOf(AskNodeOf(vm, () => client.DetailOf(vm))?.Disks.OrEmpty().Select(d => d.Image).FirstOrDefault());
+    private static string? UserOf(VmSpecs specs, VmSummary vm) =>
+        SshCommand.UserOf((string?)(AskNodeOf(vm, () => specs.Of(vm))?["disks"] as JsonArray)?.FirstOrDefault()?["image"]);
 
-    private static T? AskNodeOf<T>(VmSummary vm, Func<T> ask)
+    private static T? AskNodeOf<T>(VmSummary vm, Func<T?> ask)
         where T : class
     {
         try

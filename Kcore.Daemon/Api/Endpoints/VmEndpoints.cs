@@ -4,6 +4,7 @@ using Kcore.Daemon.Catalog;
 using Kcore.Daemon.Events;
 using Kcore.Daemon.Operations.Diagnosis;
 using Kcore.Daemon.Operations.Placement;
+using Kcore.Daemon.Operations.Reports;
 using Kcore.Daemon.Peers.Forwarding;
 using Kcore.Daemon.Requests;
 using Kcore.Daemon.Vms.Commands;
@@ -19,7 +20,7 @@ namespace Kcore.Daemon.Api.Endpoints;
 /// <summary>The routes that create, show, change and delete VMs.</summary>
 internal sealed class VmEndpoints(
     VmRoutes vmRoutes, VmCreation creation, VmService vms, LocalVms locals, VmReports reports, VmChanges settings, VmRename rename,
-    VmNicService nics, VmDoctor doctor, BackupReports backups, CatalogHub catalog) : IApiEndpoints
+    VmNicService nics, VmDoctor doctor, BackupReports backups, SpecLists specs, CatalogHub catalog) : IApiEndpoints
 {
     public IEnumerable<ApiRoute> Declare() =>
     [
@@ -27,6 +28,9 @@ internal sealed class VmEndpoints(
             "Lists the VMs of the cluster by name. `untilRestart` has the size of a running guest if that of the VM was changed. `protected` is false if "
             + "the VM should be protected, but is not now.")
             .Answers(_ => List()).Shows(Shown.Guests),
+        Get<VmSpecReport>(Viewer, "/v1/vm-specs?local!", "listVmSpecs",
+            "Lists the `spec` of all VMs, as `getVm` has it, with one request to each node.")
+            .Answers(call => specs.ListAsync(call.Flag("local"), call.Caller, call.Token)).Shows(Shown.Specs),
         Post<CreateVmRequest, VmProgress>(Operator,
             "/v1/vms?dryRun!&update!&pull!&replaces&plannedNetwork*&plannedDisk!&plannedAddresses!&plannedBytes", "createVm",
             "Creates a VM. `update` changes an existing VM to match, and moves it if `targetNode` is another node. With `anyNode`, Kcore chooses the "

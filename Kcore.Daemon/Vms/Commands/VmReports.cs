@@ -31,6 +31,7 @@ internal sealed class VmReports(
     DeviceService devices, VmAddresses addresses, HomeNamespace home, TimeProvider time)
 {
     private static readonly TimeSpan EchoTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan EchoInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly DiskStore _disks = new(directories);
     private readonly SnapshotDisks _snapshots = new(directories);
@@ -96,6 +97,9 @@ internal sealed class VmReports(
 
     public VmReceipt Receipt(string verb, VmRecord vm, ImmutableArray<string> fields) => new(verb, Summarise(vm), fields, []);
 
+    public IEnumerable<VmSpecInfo> Specs() =>
+        table.Current.Current.Records.Values.Where(vm => vm.IsHere).Select(vm => new VmSpecInfo(vm.Name, self.Name, SpecOf(vm)));
+
     public VmDetail Describe(VmRecord vm)
     {
         VmStatus status = locals.Of(vm).Status.Current;
@@ -156,8 +160,7 @@ internal sealed class VmReports(
             Warnings = [.. WarningsOf(vm), .. new[] { OrderWarning(vm), addresses.ProblemOf(vm) }.OfType<string>()],
             Devices = devices.Of(vm),
             Progress = status.Progress,
-            Spec = vm.Phase == VmPhase.Unreadable ? null
-                : VmRequest.Of(vm, self.Name, vm.Protection?.Chosen is { } copy ? catalog.Current.Current.NameOf(copy) : null),
+            Spec = SpecOf(vm),
             InstanceId = nics.InstanceOf(vm),
             Uuid = vm.Identity?.Uuid.ToString(),
             Layout = VmLayouts.Of(vm),
@@ -226,6 +229,10 @@ internal sealed class VmReports(
         return new VmPing(address, answers, summary.State, summary.Reason);
     }
 
+    private CreateVmRequest? SpecOf(VmRecord vm) => vm.Phase == VmPhase.Unreadable
+        ? null
+        : VmRequest.Of(vm, self.Name, vm.Protection?.Chosen is { } copy ? catalog.Current.Current.NameOf(copy) : null);
+
     private static VmGroupInfo InfoOf(Group group) => new(group.Name, group.Spec.Allow) { Outgoing = group.Spec.Outgoing };
 
     private bool? IsLearnt(VmRecord vm) =>
@@ -242,6 +249,8 @@ internal sealed class VmReports(
         return await TimeLimit.TryAsync(
             async limited =>
             {
+                // A booting guest may miss the first ping, and a user waits for it.
+                await using ITimer repeats = time.CreateTimer(_ => socket.TrySend(address), null, EchoInterval, EchoInterval);
                 while (!address.Equals(await socket.ReceiveAsync(limited)))
                 {
                     // Another host has answered, or reports an error.

@@ -17,7 +17,8 @@ public sealed class RoleTests
 {
     /// <summary>The operations of each role, written down independently of <see cref="RouteTable"/>. All others are for admins.</summary>
     private const string Viewing = """
-        logIn logOut whoAmI listVms getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
+        logIn logOut whoAmI listVms listVmSpecs
+        getVm pingVm listDisks listSnapshots listImages listSchedules listBackups listGroups getGroup listNetworks getNetwork
         listAddresses listNics listNodes getNode getCluster getVersion getOpenApi getStatus getDoctor getDigest getUsage getUsageHistory streamEvents
         listEvents getTimeline listPorts listStorages diagnoseVm listTasks listFindings setPassword listLogins deleteLogin
         offerTotp setTotp
@@ -145,7 +146,8 @@ public sealed class RoleTests
         await AllAsync(shop, 400, Invalid.Split('\n'));
         await Until.SeenAsync("events name the operator", async () =>
             (await shop.SendAsync("GET /v1/events")).Text is var text && text.Contains("\"user\":\"shop\"", StringComparison.Ordinal) ? null : text);
-        foreach (string list in (string[])["vms", "nics", "disks", "disks?local=true", "snapshots", "tasks", "events", "events/recent?all=true"])
+        foreach (string list in (string[])
+            ["vms", "vm-specs", "nics", "disks", "disks?local=true", "snapshots", "tasks", "events", "events/recent?all=true"])
         {
             string text = (await shop.SendAsync($"GET /v1/{list}")).Text;
             Assert.Contains("shop-1", text, StringComparison.Ordinal);
@@ -156,6 +158,8 @@ public sealed class RoleTests
         {
             Assert.NotNull((await root.SendAsync($"GET /v1/vms/{vm}")).Json["spec"]![secret]);
             Assert.Null((await viewer.SendAsync($"GET /v1/vms/{vm}")).Json["spec"]![secret]);
+            Assert.Contains(secret, (await root.SendAsync("GET /v1/vm-specs")).Text, StringComparison.Ordinal);
+            Assert.DoesNotContain(secret, (await viewer.SendAsync("GET /v1/vm-specs")).Text, StringComparison.Ordinal);
         }
     }
 
