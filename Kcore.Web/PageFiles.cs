@@ -52,7 +52,7 @@ public static class PageFiles
         return true;
     }
 
-    private static bool AcceptsGzip(string? header) => (header ?? "").Split(',').Any(item =>
+    public static bool AcceptsGzip(string? header) => (header ?? "").Split(',').Any(item =>
         StringWithQualityHeaderValue.TryParse(item, out StringWithQualityHeaderValue? coding)
         && coding.Quality is null or > 0
         && string.Equals(coding.Value, "gzip", StringComparison.OrdinalIgnoreCase));

@@ -106,6 +106,12 @@ internal sealed class DaemonProxy(string socket) : IDisposable
             }
         }
 
+        if (PolledAnswer.Applies(context.Request, answer))
+        {
+            await PolledAnswer.SendAsync(context, await answer.Content.ReadAsByteArrayAsync(token));
+            return;
+        }
+
         await using Stream body = await answer.Content.ReadAsStreamAsync(token);
         if (answer.StatusCode == HttpStatusCode.SwitchingProtocols)
         {

@@ -18,6 +18,8 @@ type Values = Record<string, string | number | boolean | string[] | undefined>;
 /** A daemon that hangs accepts requests, but never answers. */
 const READ_TIMEOUT = 20_000;
 
+const UNCHANGED = 304;
+
 export function routeOf(operation: string) {
   const route = ROUTES[operation];
   if (!route) throw new Refusal({ message: `the web UI does not know the operation ${operation}` });
@@ -36,15 +38,15 @@ export function urlOf(operation: string, params: object) {
 }
 
 /** Sends a request without checking its types, and returns the response unless it is a refusal. */
-export async function send(operation: string, params: object, body?: unknown, signal?: AbortSignal) {
+export async function send(operation: string, params: object, body?: unknown, signal?: AbortSignal, knownTag?: string | null) {
   const isFile = body instanceof Blob;
   const response = await request(urlOf(operation, params), {
     method: routeOf(operation).method,
-    headers: { "Content-Type": isFile ? "application/octet-stream" : "application/json" },
+    headers: { "Content-Type": isFile ? "application/octet-stream" : "application/json", ...knownTag && { "If-None-Match": knownTag } },
     body: isFile ? body : JSON.stringify(body),
     signal,
   });
-  if (response.ok) return response;
+  if (response.ok || response.status === UNCHANGED) return response;
   throw new Refusal(problemIn(await response.text(), response.status));
 }
 
@@ -62,6 +64,16 @@ export const announceChange = () => dispatchEvent(new Event("changed"));
 
 export async function get<O extends Operation>(operation: O, params: Params<O>, timeout = READ_TIMEOUT) {
   return await (await send(operation, params, undefined, AbortSignal.timeout(timeout))).json() as Result<O>;
+}
+
+/** Returns a function that reads an answer as text. The server sends it only if it has changed. */
+export function poller(operation: Operation, params: object) {
+  let last: { tag: string | null; text: string } | undefined;
+  return async () => {
+    const response = await send(operation, params, undefined, AbortSignal.timeout(READ_TIMEOUT), last?.tag);
+    if (!last || response.status !== UNCHANGED) last = { tag: response.headers.get("ETag"), text: await response.text() };
+    return last.text;
+  };
 }
 
 /** Requests a change that the daemon answers at once. */

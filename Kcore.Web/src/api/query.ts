@@ -2,7 +2,7 @@
 
 import { signal, type Signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { Refusal, get, urlOf } from "./client";
+import { Refusal, poller, urlOf } from "./client";
 import type { Operation, Params, Result } from "./types";
 
 /** Without both members, the first answer has not arrived. After an error, the value is the last one that was read. */
@@ -27,7 +27,7 @@ class Query<T> {
   private isStale = false;
   private text = "";
 
-  constructor(private readonly read: () => Promise<T>, private readonly asksAllNodes: boolean) { }
+  constructor(private readonly read: () => Promise<string>, private readonly asksAllNodes: boolean) { }
 
   /** Reads the answer unless it is fresh. `isChanged` means that the user has changed something, and waits for the result. */
   refresh(isChanged = false, interval = INTERVAL) {
@@ -40,8 +40,8 @@ class Query<T> {
     [this.isAsking, this.isStale, this.askedAt] = [true, false, performance.now()];
     try {
       // An equal answer keeps its identity, so that nothing is drawn again.
-      const value = await this.read(), text = JSON.stringify(value);
-      if (text !== this.text) this.answer.value = { value };
+      const text = await this.read();
+      if (text !== this.text) this.answer.value = { value: JSON.parse(text) as T };
       this.text = text;
     } catch (error) {
       const isGone = error instanceof Refusal && error.problem.code === "NotFound";
@@ -60,7 +60,7 @@ function queryOf<O extends Operation>(operation: O, params: Params<O>) {
   if (!queries.has(key)) {
     const unused = [...queries].filter(([, query]) => query.users === 0);
     for (const [old] of unused.slice(0, -UNUSED_MAX)) queries.delete(old);
-    queries.set(key, new Query(() => get(operation, params), ALL_NODES.includes(operation)));
+    queries.set(key, new Query(poller(operation, params), ALL_NODES.includes(operation)));
   }
   return queries.get(key) as Query<Result<O>>;
 }
