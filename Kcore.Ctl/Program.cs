@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using Kcore.Client;
 using Kcore.Ctl;
 using Kcore.Ctl.Cni;
 using Kcore.Ctl.Commands;
@@ -8,6 +9,11 @@ using Kcore.Ctl.Containers;
 using Kcore.Ctl.Docker;
 using Kcore.Ctl.Output;
 using Microsoft.Win32.SafeHandles;
+
+if (!string.IsNullOrWhiteSpace(Environment.GetEnvironmentVariable("KCORE_PIN")))
+{
+    HostAuthorities.Hide();
+}
 
 var utf8 = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false);
 // Open the standard streams without Console.Out, which would load the terminal database and slow down the start.

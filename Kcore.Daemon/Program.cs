@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
+using Kcore.Client;
 using Kcore.Contracts;
 using Kcore.Daemon;
 using Kcore.Daemon.Api;

@@ -2,14 +2,14 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
-namespace Kcore.Daemon.Hosting;
+namespace Kcore.Client;
 
 /// <summary>
-/// The certificate authorities that this host trusts. Only downloads need them, because streams between nodes trust the cluster's own authorities. But .NET
-/// reads all of them before the first TLS stream of any kind, which took a quarter of the processor time of a start. So they are hidden from .NET and read
+/// The certificate authorities that this host trusts. Streams between nodes and servers with a pin do not need them. But .NET reads all
+/// of them before the first TLS stream of any kind, which takes longer than a command of kctl. So they are hidden from .NET, and read
 /// here when a download needs them.
 /// </summary>
-internal static class HostAuthorities
+public static class HostAuthorities
 {
     // The variables and the defaults of OpenSSL (SSL_CTX_set_default_verify_paths(3)) on Debian.
     private const string FileVariable = "SSL_CERT_FILE";
@@ -35,7 +35,7 @@ internal static class HostAuthorities
     public static X509ChainPolicy MakePolicy() => MakePolicy(
         Environment.GetEnvironmentVariable(FileVariable) ?? DefaultFile, Environment.GetEnvironmentVariable(DirectoryVariable) ?? DefaultDirectory);
 
-    internal static X509ChainPolicy MakePolicy(string file, string directories)
+    public static X509ChainPolicy MakePolicy(string file, string directories)
     {
         var policy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
         policy.CustomTrustStore.AddRange(Read(file, directories));
