@@ -11,7 +11,8 @@ namespace Kcore.Daemon.Vms.Images;
 /// Whether a name is an alias of the catalogue. Other images must not use such a name, because names in the cache take precedence over aliases.
 /// </param>
 internal sealed class ImagePull(
-    ImageFolder folder, ImageDownload download, QemuImg qemuImg, PathReader paths, ImageSource source, ImageQuery query, Func<string, bool> isAlias, TimeProvider time)
+    ImageFolder folder, ImageDownload download, QemuImg qemuImg, PathReader paths, KnownFiles known, ImageSource source, ImageQuery query,
+    Func<string, bool> isAlias, TimeProvider time)
 {
     /// <summary>An example with three is a compressed OVA with a compressed disk.</summary>
     private const int LayersMax = 3;
@@ -34,7 +35,9 @@ internal sealed class ImagePull(
         bool isKept = source is not ImageSource.HostFile;
         try
         {
-            return await ReadAsync(progress, token);
+            return await (source is ImageSource.HostFile file && query is { Format: null, Sha256: null }
+                ? ReadUnlessKnownAsync(file, progress, token)
+                : ReadAsync(progress, token));
         }
         catch (RefusedException e)
         {
@@ -58,6 +61,27 @@ internal sealed class ImagePull(
                 _part.Delete();
             }
         }
+    }
+
+    private async Task<CachedImage> ReadUnlessKnownAsync(
+        ImageSource.HostFile file, Action<TransferProgress> progress, CancellationToken token)
+    {
+        FileStamp stamp = await paths.StampAsync(file.Path, file.Caller, token);
+        ImageDigest? digest = known.Find(stamp);
+        CachedImage? image = digest is null ? null : FromCache(digest);
+        if (image is not null)
+        {
+            return image;
+        }
+
+        bool isSettled = known.IsSettled(stamp);
+        image = await ReadAsync(progress, token);
+        if (isSettled && stamp == await paths.StampAsync(file.Path, file.Caller, token))
+        {
+            known.Remember(stamp, ImageDigest.TryParse(image.Sha256)!);
+        }
+
+        return image;
     }
 
     private async Task<CachedImage> ReadAsync(Action<TransferProgress> progress, CancellationToken token)

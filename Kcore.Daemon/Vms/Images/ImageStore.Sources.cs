@@ -80,7 +80,7 @@ internal sealed partial class ImageStore
 
     private async Task<CachedImage> PullAsync(ImageSource source, ImageQuery query, Action<TransferProgress>? progress, CancellationToken token)
     {
-        var pull = new ImagePull(Folder(), _download, new QemuImg(time), new PathReader(time), source, query, IsAlias, time);
+        var pull = new ImagePull(Folder(), _download, new QemuImg(time), new PathReader(time), _known, source, query, IsAlias, time);
         return Changed(pull.FromCache()) ?? await _pulls.JoinAsync(
             pull.Key, source.Name, source.Place, async (report, stop) => Announced(await pull.RunAsync(report, stop)), progress, token);
     }

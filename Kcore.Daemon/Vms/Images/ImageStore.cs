@@ -22,6 +22,7 @@ internal sealed partial class ImageStore(
 {
     private readonly string _directory = Path.GetFullPath(directory);
     private readonly ImageDownload _download = new(transport, time, new Random());
+    private readonly KnownFiles _known = new(time);
     private readonly SharedPulls _pulls = new(time);
     private readonly Lock _lock = new();
     private ImageFolder? _folder = OpenPresent(directory, peers, time, logger);

@@ -107,6 +107,24 @@ internal sealed class PathReader(TimeProvider time)
         return found!;
     }
 
+    /// <exception cref="RefusedException">As for <see cref="PeekAsync"/>.</exception>
+    public async Task<FileStamp> StampAsync(string path, PathCaller caller, CancellationToken token)
+    {
+        string[] lines = [];
+        await RunAsync(
+            path,
+            caller,
+            "exec stat --dereference --printf='%d %i %s\\n%.9Z' /proc/self/fd/0",
+            async (output, silence) =>
+            {
+                _ = await SizeAsync(output, silence);
+                using var reader = new StreamReader(output, leaveOpen: true);
+                lines = (await reader.ReadToEndAsync(silence.Token)).Split('\n');
+            },
+            token);
+        return new FileStamp(lines[0], decimal.Parse(lines[1], CultureInfo.InvariantCulture));
+    }
+
     /// <param name="print">The commands that print the content from standard input.</param>
     /// <param name="read">Reads the output.</param>
     private async Task RunAsync(string path, PathCaller caller, string print, Func<Stream, TimeLimit, Task> read, CancellationToken token)

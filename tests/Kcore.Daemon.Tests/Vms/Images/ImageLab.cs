@@ -39,6 +39,9 @@ internal sealed class ImageLab : IAsyncDisposable
     /// <summary>Applies from the next <see cref="Restart"/> on.</summary>
     public string Node { get; set; } = "node-a";
 
+    /// <summary>Applies from the next <see cref="Restart"/> on.</summary>
+    public TimeProvider Time { get; set; } = TimeProvider.System;
+
     public string Cache => Path.Combine(_directory, "vm", "images");
 
     private string Additions => Path.Combine(_directory, "images.d");
@@ -108,7 +111,7 @@ internal sealed class ImageLab : IAsyncDisposable
         new ImageCatalogue(At("missing.yaml"), Additions),
         Node,
         new EventLog(_database, TimeProvider.System, "node-a", NullLogger.Instance),
-        TimeProvider.System,
+        Time,
         NullLogger.Instance,
         Server.Trusting(),
         Peers);
