@@ -61,7 +61,7 @@ public sealed class WatchingTests
 
     [Theory]
     [InlineData("is dead", "back", "events", "--since", "87600h")]
-    [InlineData("back", "is dead", "events", "--tail", "1")]
+    [InlineData("back", "is dead", "events", "--tail", "1", "--since", "87600h")]
     [InlineData("", "back", "get", "events", "--since", "5m")]
     public void Events_are_chosen_by_age_and_number(string shown, string hidden, params string[] words)
     {
@@ -72,6 +72,23 @@ public sealed class WatchingTests
         {
             Assert.DoesNotContain(hidden, output, StringComparison.Ordinal);
         }
+    }
+
+    [Theory]
+    [InlineData("1", "GET /v1/events?since=7")]
+    [InlineData("2", "GET /v1/events")]
+    public void The_last_events_are_read_without_the_older_ones_unless_the_list_has_too_few(string count, string request)
+    {
+        string recent = $$"""{"events":[{{Events.Split('\n')[1]}}],"missing":[]}""";
+        using var daemon = new FakeDaemon(line => Reply(
+            line.Contains("nodes", StringComparison.Ordinal) ? Samples.Nodes
+            : line.Contains("recent", StringComparison.Ordinal) ? recent : Events));
+
+        (_, string output, _) = Kctl.Run(daemon.Path, "events", "--tail", count);
+
+        Assert.Contains(request, daemon.Requests);
+        Assert.Contains("back", output, StringComparison.Ordinal);
+        Assert.Equal(count == "2", output.Contains("is dead", StringComparison.Ordinal));
     }
 
     [Fact]

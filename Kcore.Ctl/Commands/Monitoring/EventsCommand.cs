@@ -106,7 +106,7 @@ internal static class EventsCommand
         DateTimeOffset from = Begin(session, since, count);
         Queue<Reply<EventInfo>> kept = [];
         long last = 0;
-        session.Client.StreamEvents(since is not null && IsSequence(since) ? since : null, follow: false, line =>
+        session.Client.StreamEvents(since is null ? BeforeTail(session, count) : IsSequence(since) ? since : null, follow: false, line =>
         {
             EventInfo e = line.Value;
             last = e.Sequence;
@@ -126,6 +126,13 @@ internal static class EventsCommand
 
         session.Out.Flush();
         return last.ToString(CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Returns the number of the event before the last ones, so that the daemon need not send all. Null if it must.</summary>
+    private static string? BeforeTail(Session session, int? count)
+    {
+        ImmutableArray<EventInfo> last = count is > 0 and <= Limit ? session.Client.ListEvents(limit: count).Value.Events.OrEmpty() : [];
+        return last.Length > 0 && last.Length == count ? (last[0].Sequence - 1).ToString(CultureInfo.InvariantCulture) : null;
     }
 
     /// <summary>Writes the latest events of all nodes, ordered by time.</summary>
