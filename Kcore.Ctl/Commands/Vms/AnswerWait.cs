@@ -10,7 +10,8 @@ internal static class AnswerWait
     /// <summary>Enough time for the first boot on a host without KVM.</summary>
     public const string DefaultTimeout = "10m";
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    /// <summary>The shortest time between two requests. While the guest has an address, the daemon itself waits for its answer.</summary>
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Maximum time to wait for the address of a running VM, if its node gives a reason why it will not learn it.</summary>
     private static readonly TimeSpan AddressMax = TimeSpan.FromSeconds(30);
@@ -34,6 +35,7 @@ internal static class AnswerWait
         long? unaddressed = null;
         while (true)
         {
+            long asked = surroundings.Time.GetTimestamp();
             try
             {
                 VmPing ping = session.Client.PingVm(vm).Value;
@@ -90,7 +92,8 @@ internal static class AnswerWait
                 progress.Show($"VM '{vm}': waiting for {waitingFor}, {elapsed.TotalSeconds:0} s");
             }
 
-            surroundings.Pause(Interval);
+            TimeSpan rest = Interval - surroundings.Time.GetElapsedTime(asked);
+            surroundings.Pause(rest > TimeSpan.Zero ? rest : TimeSpan.Zero);
             if (surroundings.Interrupted.IsCancellationRequested)
             {
                 throw Interrupted(vm);

@@ -366,6 +366,12 @@ internal sealed partial class ClusterLoop
             {
                 case MeetingOutcome.Yield when knowsUse:
                     await parts.Consensus.DissolveAsync(other.Id, token);
+                    if (parts.Consensus.DissolvedInto is not null)
+                    {
+                        _rendezvous.AddUrgent(encounter.Endpoint);
+                        Wake();
+                    }
+
                     break;
                 case MeetingOutcome.Stay:
                     parts.Identity.TokenCluster = null;

@@ -33,7 +33,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// </summary>
     private static readonly TimeSpan UndecidedBeforeFollowing = TimeSpan.FromSeconds(10);
 
-    private static readonly TimeSpan Linger = TimeSpan.FromSeconds(1);
+    /// <summary>Gossip sends a departure at once, and again within this time. Others learn it from the log.</summary>
+    private static readonly TimeSpan Linger = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long two copies of a node may take to contact each other. They normally need a few iterations.</summary>
     private static readonly TimeSpan TwinMetWithin = TimeSpan.FromSeconds(15);
@@ -51,6 +52,8 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     };
     private readonly Channel<Caller> _callers = Channel.CreateBounded<Caller>(
         new BoundedChannelOptions(256) { FullMode = BoundedChannelFullMode.DropOldest });
+
+    private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(1);
 
     /// <summary>Clusters of this node that have dissolved. Members that have not noticed it yet would admit this node again.</summary>
     private ImmutableArray<UInt128> _ended = [];
@@ -140,6 +143,9 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// <inheritdoc cref="ViewPace.Hurry"/>
     public void HurryViews() => _gossip?.Hurry();
 
+    /// <summary>Begins the next iteration at once, because a user waits for it. Thread-safe.</summary>
+    public void Wake() => _wakes.Writer.TryWrite(true);
+
     /// <summary>Requests a restart of everything within about two seconds. The new start uses only the data that the identity keeps.</summary>
     public void Reset() => _resetAsked = true;
 
@@ -148,7 +154,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
 
     public async Task RunAsync(CancellationToken stoppingToken)
     {
-        var sightings = new SightingFeed(parts.Discovery?.Sightings, _rendezvous, Neighbours, Now);
+        var sightings = new SightingFeed(parts.Discovery?.Sightings, _wakes.Reader, _rendezvous, Neighbours, Now);
         while (!stoppingToken.IsCancellationRequested)
         {
             if (parts.Identity.Departure is not Departure.None and var departure)
@@ -299,6 +305,7 @@ internal sealed partial class ClusterLoop(ClusterLoopParts parts) : IOwnFacts
     /// <summary>Contacts the nodes seen on the LAN. After a change of keys, some of them may accept this node now.</summary>
     private void LookAround()
     {
+        _rendezvous.RetrySeeds();
         foreach (Neighbour neighbour in Neighbours.Current)
         {
             _rendezvous.Add(neighbour.Sighting, Now());

@@ -104,6 +104,15 @@ internal sealed partial class Rendezvous(PeerConnector connector, NodeId self, R
         _candidates.GetValueOrDefault(endpoint)?.NextTry = TimeSpan.Zero;
     }
 
+    /// <summary>Ends the pauses of the configured addresses, because they may accept this node now.</summary>
+    public void RetrySeeds()
+    {
+        foreach (Candidate seed in _candidates.Values.Where(candidate => candidate.IsSeed))
+        {
+            seed.NextTry = TimeSpan.Zero;
+        }
+    }
+
     /// <summary>Adds the address of a node that is about to join this cluster. It is greeted only if it does not arrive.</summary>
     public void Expect(IPEndPoint endpoint, TimeSpan now)
     {

@@ -54,7 +54,7 @@ internal sealed class NodeDepartures(
     private static readonly TimeSpan VoteTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LogTimeout = TimeSpan.FromSeconds(8);
     private static readonly TimeSpan KernelTimeout = TimeSpan.FromSeconds(8);
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(50);
 
     // Serializes the calls, because two calls that change the duty of the node would undo each other.
     private readonly SemaphoreSlim _turn = new(1, 1);
@@ -118,6 +118,7 @@ internal sealed class NodeDepartures(
         ImmutableArray<string> warnings = [.. LeftBehind(now), .. LostSecrets.Of(self.Name, now.View)];
         await RemoveAsync(request.Force, before);
         identity.Depart();
+        cluster.Wake();
         events.Add(EventTypes.NodeLeft, $"node {self.Name} has left its cluster", self.Id.ToString());
         await TryAsync(t => cluster.State.WhenAsync(s => s.Phase != ClusterPhase.Member, t), LogTimeout, token);
         await KernelIsEmptyAsync(token);

@@ -98,6 +98,7 @@ internal sealed class KeySearch(
         {
             bool isStored = keys.TryAdopt(own => KeyAdoption.ByToken(own, answer.Keys));
             held.Change(joining, now => now with { IsUsed = isStored });
+            cluster.Wake();
         }
         else if (answer.Verdict != KeyVerdict.NotYet)
         {

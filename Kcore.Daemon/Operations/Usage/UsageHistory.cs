@@ -39,7 +39,7 @@ internal sealed class UsageHistory(
 
     protected override async Task CheckAsync(Watch read, CancellationToken token)
     {
-        UsageReading now = await meter.ReadAsync(token);
+        UsageReading now = await meter.SampleAsync(token);
         if (_last is null)
         {
             using Lock.Scope one = _turn.EnterScope();

@@ -26,7 +26,10 @@ internal sealed class UsageMeter(
     private UsageReading? _last;
     private NodeUsage? _usage;
 
-    /// <summary>Returns the usage since the previous call. Waits one second if that was too long ago.</summary>
+    /// <summary>The last two results of <see cref="SampleAsync"/>, the newer one first.</summary>
+    private volatile UsageReading[] _samples = [];
+
+    /// <summary>Returns the usage since the previous call, or else since a recent sample. Waits one second if there is neither.</summary>
     public async Task<NodeUsage> MeasureAsync(CancellationToken token)
     {
         using Turn turn = await Turn.TakeAsync(_turn, token);
@@ -37,6 +40,11 @@ internal sealed class UsageMeter(
         }
 
         if (_last is null || now.At - _last.At > Longest)
+        {
+            _last = Array.Find(_samples, sample => now.At - sample.At >= Shortest && now.At - sample.At <= Longest + (2 * Shortest));
+        }
+
+        if (_last is null)
         {
             _last = now;
             await Task.Delay(Shortest, time, token);
@@ -49,10 +57,12 @@ internal sealed class UsageMeter(
 
     public void Dispose() => _turn.Dispose();
 
-    public async Task<UsageReading> ReadAsync(CancellationToken token)
+    /// <summary>Takes the regular reading for the charts.</summary>
+    public async Task<UsageReading> SampleAsync(CancellationToken token)
     {
-        await hypervisors.RefreshAsync(token);
-        return Read();
+        UsageReading now = await ReadAsync(token);
+        _samples = [now, .. _samples.Take(1)];
+        return now;
     }
 
     /// <summary>The counters of the disks are those of the last <see cref="ReadAsync"/>.</summary>
@@ -99,6 +109,12 @@ internal sealed class UsageMeter(
             Guests = guests.ToImmutable(),
             Cards = devices.Where(device => IsCard(device.Key)).ToImmutableDictionary(StringComparer.Ordinal),
         };
+    }
+
+    private async Task<UsageReading> ReadAsync(CancellationToken token)
+    {
+        await hypervisors.RefreshAsync(token);
+        return Read();
     }
 
     /// <summary>Bridges, bonds, VLANs and tunnels would count bytes twice. The card of a host in a container has no hardware.</summary>
