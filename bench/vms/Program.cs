@@ -33,6 +33,8 @@ var options = ProgramArguments.Read(args, "Measures and checks VMs. 'faults' and
     Seed: line.Number("--seed", 1, "storm, everyday: the seed"),
     Gibibytes: line.Number("--gibibytes", 4, "big, storage, import, upload: size of the data"),
     Seconds: line.Number("--seconds", 3, "writes: duration of each measurement"),
+    FlushMilliseconds: line.Number("--flush-ms", 0, "writes: time that each flush of a drive takes", least: 0),
+    Megabits: line.Number("--megabits", 0, "big: speed of the LAN per second, or 0 for no limit", least: 0),
     Lans: line.Number("--lans", 1, "protect: clusters that share the power cuts"),
     Cuts: line.Number("--cuts", 50, "protect: power cuts of the VM's host, or 0", least: 0),
     SiteCuts: line.Number("--site-cuts", 20, "protect: power cuts of all hosts, or 0", least: 0),
@@ -47,7 +49,7 @@ if (words.Contains("protect"))
 
 if (words.Contains("writes"))
 {
-    return await Writes.RunAsync(options.Rounds, options.Seconds);
+    return await Writes.RunAsync(options.Rounds, options.Seconds, options.FlushMilliseconds);
 }
 
 if (words.Contains("storm"))
@@ -81,6 +83,7 @@ if (words.Remove("storage"))
 if (words.Remove("big"))
 {
     await using VmLab three = await VmLab.CreateAsync(nodes: 3);
+    await (options.Megabits > 0 ? three.LimitAsync(options.Megabits) : Task.CompletedTask);
     await MemoryAsync(three, "after its start");
     int damaged = await new Big(three, options.Gibibytes).RunAsync([.. words.Where(word => word != "memory")]);
     await MemoryAsync(three, "after this work");

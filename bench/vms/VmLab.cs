@@ -48,7 +48,7 @@ internal sealed class VmLab : IAsyncDisposable
     }
 
     /// <param name="nodes">Protection needs a third node.</param>
-    public static async Task<VmLab> CreateAsync(int nodes = 2)
+    public static async Task<VmLab> CreateAsync(int nodes = 2, DaemonSettings? settings = null)
     {
         string image = await ImageAsync();
         NodeLan lan = await NodeLan.CreateAsync(nodes);
@@ -56,7 +56,7 @@ internal sealed class VmLab : IAsyncDisposable
         {
             foreach (LanNode node in lan.Nodes)
             {
-                node.Start();
+                node.Start(settings);
             }
 
             await NodeLan.OneClusterAsync(lan.Nodes, TimeSpan.FromMinutes(2));
@@ -84,6 +84,10 @@ internal sealed class VmLab : IAsyncDisposable
     /// <summary>Waits until the manually started copy of a VM serves HTTP.</summary>
     public Task HandMadeServesAsync(TestVm model, TimeSpan within) => Until.SeenAsync(within, "the VM started by hand serves", async () =>
         (await Netns.ExecAsync(HandGuest, "curl", "--silent", "--fail", "--noproxy", "*", "--max-time", "2", $"http://{model.Address}/")) is { ExitCode: 0 } ? null : "no answer");
+
+    /// <summary>Limits what each node and each host of the manual tunnel sends.</summary>
+    public Task LimitAsync(int megabits) => Task.WhenAll(Nodes.Select(node => node.Namespace).Concat(Tunnel.Hosts).Select(host =>
+        Command.OutputAsync("tc", $"-n {host} qdisc add dev eth0 root tbf rate {megabits}mbit burst 256k latency 20ms".Split(' '))));
 
     public static Task Run(string ns, string arguments) => Command.OutputAsync("ip", ["-n", ns, .. arguments.Split(' ')]);
 

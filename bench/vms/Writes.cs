@@ -13,7 +13,7 @@ namespace Kcore.Bench.Vms;
 /// Compares the writes to a protected disk with those to a disk without protection, and to a quorum node that was made by hand and sends to qemu-nbd with TLS.
 /// An emulated guest is too slow to show the difference. So fio takes its place, through an NBD export of the VM's own QEMU.
 /// </summary>
-internal sealed class Writes(VmLab lab)
+internal sealed class Writes(VmLab lab, SlowDrives? drives)
 {
     private const string Port = "10809";
     private const string Device = "/machine/peripheral/disk0/virtio-backend";
@@ -32,7 +32,7 @@ internal sealed class Writes(VmLab lab)
 
     /// <param name="seconds">The duration of one measurement.</param>
     /// <returns>The exit code: 2 without fio.</returns>
-    public static async Task<int> RunAsync(int rounds, int seconds)
+    public static async Task<int> RunAsync(int rounds, int seconds, int flushMilliseconds)
     {
         if ((await Command.RunAsync("sh", ["-c", "fio --enghelp=nbd"])).ExitCode != 0)
         {
@@ -40,8 +40,9 @@ internal sealed class Writes(VmLab lab)
             return 2;
         }
 
-        await using VmLab three = await VmLab.CreateAsync(nodes: 3);
-        await new Writes(three).CompareAsync(rounds, seconds);
+        using SlowDrives? drives = flushMilliseconds > 0 ? await SlowDrives.CreateAsync(flushMilliseconds) : null;
+        await using VmLab three = await VmLab.CreateAsync(nodes: 3, new DaemonSettings { Variables = [.. drives?.Variables ?? []] });
+        await new Writes(three, drives).CompareAsync(rounds, seconds);
         return 0;
     }
 
@@ -70,7 +71,7 @@ internal sealed class Writes(VmLab lab)
             "netns", "exec", Peer.Namespace, "qemu-nbd", "--persistent", "--format=raw", "--cache=writeback", $"--bind={Peer.Address}", $"--port={Port}",
             "--object", Credentials("server", lab.Directory).ToJsonString(), "--tls-creds=key", far,
         ];
-        await using var serving = BackgroundProcess.Start("ip", server, far + ".log");
+        await using var serving = BackgroundProcess.Start("ip", server, far + ".log", drives?.Variables);
         await Until.SeenAsync("qemu-nbd listens", async () =>
             (await Netns.ExecAsync(Peer.Namespace, "ss", "-Hltn", $"sport = :{Port}")).Stdout.Length > 0 ? null : $"it has ended: {serving.HasExited}");
         await AddQuorumAsync(quorum);
@@ -99,6 +100,11 @@ internal sealed class Writes(VmLab lab)
             string cells = string.Concat(vms.Select(vm => $"{measured[vm].Rate.Median,12:N0}{measured[vm].Busy.Median,7:0} µs"));
             Console.WriteLine($"{name,-26}{cells}");
             Goal.AtLeast($"{name}, protected / quorum", ratio, goal);
+            if (drives is not null && options.Contains("--fsync", StringComparison.Ordinal))
+            {
+                double slowdown = measured[plain].Rate.Median / measured[guarded].Rate.Median;
+                Goal.AtMost("time of a commit, protected / no protection", slowdown, 1.1);
+            }
         }
 
         VmCopyInfo? copy = (await lab.Node.VmAsync(guarded.Name)).Copy;
