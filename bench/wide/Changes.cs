@@ -1,4 +1,3 @@
-using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Wide;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using Kcore.TestKit;
 using Kcore.TestKit.Lan;
 
 namespace Kcore.Bench.Wide;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Text.RegularExpressions;
 using Kcore.TestKit;
-using Kcore.TestKit.Faults;
 using Kcore.TestKit.Lan;
 using Kcore.TestKit.Processes;
 using Kcore.TestKit.Vms;

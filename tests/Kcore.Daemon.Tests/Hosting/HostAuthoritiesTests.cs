@@ -1,6 +1,5 @@
 using System.Security.Authentication;
 using Kcore.Client;
-using Kcore.Daemon.Hosting;
 using Kcore.Daemon.Tests.Vms.Images;
 
 namespace Kcore.Daemon.Tests.Hosting;
