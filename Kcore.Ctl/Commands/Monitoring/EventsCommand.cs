@@ -106,7 +106,13 @@ internal static class EventsCommand
         DateTimeOffset from = Begin(session, since, count);
         Queue<Reply<EventInfo>> kept = [];
         long last = 0;
-        session.Client.StreamEvents(since is null ? BeforeTail(session, count) : IsSequence(since) ? since : null, follow: false, line =>
+        string? after = since switch
+        {
+            null => BeforeTail(session, count),
+            _ when IsSequence(since) => since,
+            _ => null,
+        };
+        session.Client.StreamEvents(after, follow: false, line =>
         {
             EventInfo e = line.Value;
             last = e.Sequence;
